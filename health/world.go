@@ -21,7 +21,7 @@ type World interface {
 // never is a time that World.Clock does not reach.
 const never = time.Duration(math.MaxInt64)
 
-// timedConn replaces each deadline for reads that the client library sets by one on a World's clock.
+// timedConn replaces each deadline that the client library sets by one on a World's clock.
 type timedConn struct {
 	net.Conn
 	world   World
@@ -29,9 +29,14 @@ type timedConn struct {
 }
 
 // SetReadDeadline implements net.Conn.
-func (c timedConn) SetReadDeadline(t time.Time) error {
-	if !t.IsZero() {
-		t = c.world.Now().Add(c.timeout())
+func (c timedConn) SetReadDeadline(t time.Time) error { return c.Conn.SetReadDeadline(c.replace(t)) }
+
+// SetWriteDeadline implements net.Conn.
+func (c timedConn) SetWriteDeadline(t time.Time) error { return c.Conn.SetWriteDeadline(c.replace(t)) }
+
+func (c timedConn) replace(deadline time.Time) time.Time {
+	if deadline.IsZero() {
+		return deadline
 	}
-	return c.Conn.SetReadDeadline(t)
+	return c.world.Now().Add(c.timeout())
 }

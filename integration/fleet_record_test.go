@@ -84,8 +84,9 @@ func TestServerOfAFleetOnlyLosesTheKeysThatWereUsedWhileItWasOut(t *testing.T) {
 		o.expect(follower, fmt.Sprintf("db0:keys=%d,", visible), "INFO", "keyspace")
 		o.expect(follower, "key", "RANDOMKEY")
 	}, func() {
-		o.expect(follower, ":0\r\n", append([]string{"EXISTS"}, keys[:7]...)...)
-		o.expect(member, fmt.Sprintf(":%d\r\n", len(keys)-7), append([]string{"EXISTS"}, keys...)...)
+		o.expect(follower, "new", "GET", keys[0])
+		o.expect(follower, ":0\r\n", append([]string{"EXISTS"}, keys[1:7]...)...)
+		o.expect(member, fmt.Sprintf(":%d\r\n", len(keys)-6), append([]string{"EXISTS"}, keys...)...)
 	})
 
 	o.play(func() { o.expect(follower, fmt.Sprintf("*%d\r\n", fleetKeys-len(keys)), "KEYS", "*") }, func() {

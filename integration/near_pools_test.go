@@ -47,17 +47,17 @@ func (r *ringmain) setsNearKey(t *testing.T, value string) {
 func TestNearCacheFollowsAKeyToARefugeAndBack(t *testing.T) {
 	tier.Needs(t, tier.Race)
 	t.Parallel()
-	drainWithNearCache(t, "$-1\r\n", forgetting)
+	drainWithNearCache(t, forgetting)
 }
 
 func TestNearCacheFollowsAKeyThatMoves(t *testing.T) {
 	tier.Needs(t, tier.Race)
 	t.Parallel()
-	drainWithNearCache(t, "$6\r\nrefuge\r\n")
+	drainWithNearCache(t)
 }
 
 // drainWithNearCache drains and undrains the server of a cached key. afterwards is the reply to the next read.
-func drainWithNearCache(t *testing.T, afterwards string, options ...option) {
+func drainWithNearCache(t *testing.T, options ...option) {
 	list := startRedis(t, 3)
 	proxy := start(t, servers(list...), append(options, loops(2), rerouting(soon), withAdminToken, nearCache)...)
 	proxy.setsNearKey(t, "home")
@@ -67,7 +67,7 @@ func drainWithNearCache(t *testing.T, afterwards string, options ...option) {
 	proxy.setsNearKey(t, "refuge")
 	proxy.cachesValue(t, "refuge")
 	o.must("undrain", owner)
-	expect(t, "the key after the return", dial(t, proxy.Addr()).do("GET", nearKey), afterwards)
+	expect(t, "the key after the return", dial(t, proxy.Addr()).do("GET", nearKey), "$6\r\nrefuge\r\n")
 	proxy.setsNearKey(t, "back")
 	proxy.cachesValue(t, "back")
 	if proxy.log.contains("rerouting has ended") {

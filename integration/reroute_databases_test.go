@@ -110,8 +110,8 @@ func TestDatabasesStayApartWhileTheirKeysAreRerouted(t *testing.T) {
 		expectOwnConnectionsInTheRefuge(t, c, one)
 
 		c.setOut("undrain")
-		answersWith(t, zero, "MGET "+key+"a "+key+"b", "$-1\r\n$4\r\nold0")
-		answersWith(t, one, "MGET "+key+"a "+key+"b "+key+"s", "old1\r\n$-1\r\n$-1")
+		answersWith(t, zero, "MGET "+key+"a "+key+"b", "new0\r\n$4\r\nold0")
+		answersWith(t, one, "MGET "+key+"a "+key+"b "+key+"s", "old1\r\n$4\r\nnew1\r\n$4\r\nnew1")
 
 		c.setOut("drain")
 		answersWith(t, one, "DBSIZE", ":0\r\n")

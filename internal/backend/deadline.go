@@ -92,7 +92,7 @@ func (d *deadlines) setTimer(at time.Duration) {
 // added is called for each new request. deadline is a time on the connection's clock.
 func (d *deadlines) added(deadline time.Duration) {
 	at := d.loopTime(deadline)
-	if d.timer != nil && d.at <= min(at, d.clockRead+d.c.server.opt.Request/silentPart) {
+	if d.timer != nil && d.at <= min(at, d.clockRead+d.c.server.opt.silenceCheck()) {
 		return // the timer fires early enough for this request, and to notice silence
 	}
 	if at = min(at, d.c.silentAt()); d.timer == nil || at < d.at {

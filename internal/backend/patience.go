@@ -70,9 +70,20 @@ func (s *Server) NoteWaiting() {
 	}
 }
 
+// maxSilenceCheck is the latest that a cache notices a silence, so that a longer Options.Request does not delay its reroute.
+const maxSilenceCheck = 250 * time.Millisecond
+
+// silenceCheck returns how often a silent connection is checked.
+func (o *Options) silenceCheck() time.Duration {
+	if o.Reroutes {
+		return min(o.Request/silentPart, maxSilenceCheck)
+	}
+	return o.Request / silentPart
+}
+
 // noteSilence calls NoteWaiting if the server has sent nothing for a part of the timeout, although clients await its replies.
 func (c *Conn) noteSilence(now time.Duration) {
-	if c.queue.len() > 0 && !c.queue.at(c.queue.head).blocking && now >= c.silentSince()+c.server.opt.Request/silentPart && c.hasClientRequests() {
+	if c.queue.len() > 0 && !c.queue.at(c.queue.head).blocking && now >= c.silentSince()+c.server.opt.silenceCheck() && c.hasClientRequests() {
 		c.server.NoteWaiting()
 	}
 }

@@ -59,7 +59,7 @@ func (c *Conn) silentSince() time.Duration { return max(c.lastByte, c.queue.at(c
 
 // silentAt returns when Ringmain must check again whether the connection has been silent for too long.
 func (c *Conn) silentAt() time.Duration {
-	now, pause := c.server.loop.Elapsed(), c.server.opt.Request/silentPart
+	now, pause := c.server.loop.Elapsed(), c.server.opt.silenceCheck()
 	if !c.hasSpares() && (!c.confirms() || c.queue.at(c.queue.head).blocking) {
 		return now + maxCheckInterval
 	}

@@ -239,7 +239,7 @@ type Health struct {
 	Fall int `yaml:"fall" reload:"section"`
 	// RerouteAfter is the [silence](caches.md#commands-wait) after which a server is marked down without failed checks, if the others
 	// answer meanwhile: 200ms to 1m, or 0s for never. If only Interval, Timeout or Fall is set, it is 0s. This is only for pools with
-	// on_node_down: reroute.
+	// on_node_down: reroute, whose timeouts.reroute is not 0s.
 	RerouteAfter Duration `yaml:"reroute_after" reload:"section"`
 	// Rise is the number of successful checks in a row after which a server is marked up again: 1 to 100.
 	Rise int `yaml:"rise" reload:"section"`

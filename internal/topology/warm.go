@@ -46,6 +46,8 @@ type warming struct {
 	homeTime time.Time
 	timeRead time.Duration
 	copied   int
+	// isRefused is set once the account turns out to lack a command.
+	isRefused bool
 }
 
 // warmUp copies keys to server i, which has its marker. served is the view in which they have been rerouted, and their record must be sealed
@@ -94,7 +96,7 @@ func (w *warming) copyFrom(ctx context.Context, from part) error {
 			return nil
 		}
 		writes := w.read(from, w.selectSmall(from, w.selectOwn(from, page.Keys)))
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || w.isRefused {
 			return nil
 		}
 		taken, err := w.restore(writes)
@@ -120,6 +122,10 @@ func (w *warming) ask(from part, keys []string, commands func(key string) [][]st
 		}
 	}
 	w.reader.callAll(calls)
+	w.isRefused = w.isRefused || slices.ContainsFunc(calls, func(k remote.Call) bool {
+		_, err := k.Result()
+		return remote.IsRefusal(err)
+	})
 	return calls
 }
 

@@ -36,7 +36,8 @@ type pacedRun struct {
 	// longest is the longest wait since the last call of expectWaits, and sent the time of the pending command, or 0.
 	longest, sent time.Duration
 	// falls counts how often the victim has gone out.
-	falls int
+	falls   int
+	mayFail bool // the client may get errors
 }
 
 // paceScene is played by a number of sidecars, or by a sole proxy if that is 0. edit, if not nil, changes the settings of the cache.
@@ -88,7 +89,7 @@ func (r *pacedRun) read(key string) {
 	}
 	c.done = func(_ []string, reply []byte) {
 		r.longest, r.sent = max(r.longest, r.w.Now()-r.sent), 0
-		if !resp.IsNull(reply) && r.file.Pools["main"].MaxWait() > 0 {
+		if !resp.IsNull(reply) && !r.mayFail && r.file.Pools["main"].MaxWait() > 0 {
 			r.abort(fmt.Errorf("%w: the reply is %q", errLongWait, reply))
 		}
 	}

@@ -62,7 +62,7 @@ func (r *pacedRun) isSaturated() {
 	}
 }
 
-// starves lets the victim stand still with a proxy, and for a little longer.
+// starves lets a proxy stand still, and the victim for a moment as that ends.
 func (r *pacedRun) starves() {
 	for range 3 {
 		lasts, p := r.between(400*time.Millisecond, 900*time.Millisecond), pickOne(r.sidecarRun, r.present())
@@ -73,29 +73,33 @@ func (r *pacedRun) starves() {
 	}
 }
 
+// isCutOff is about a member whose commands wait. A sole proxy that cannot connect has nobody to outvote it.
 func (r *pacedRun) isCutOff() {
-	pickOne(r.sidecarRun, r.present()).cut(650*time.Millisecond, r.cache...) // a longer one fails the dials of a sole proxy
-	if r.director.sleep(3 * time.Second); len(r.present()) > 1 {
-		pickOne(r.sidecarRun, r.present()).cut(2500*time.Millisecond, pickOne(r.sidecarRun, [][]*server{{r.victim}, r.cache})...)
-		r.director.sleep(3 * time.Second)
+	r.mayFail = true
+	for _, servers := range [][]*server{r.cache, {r.victim}} {
+		r.busy.cut(r.between(400*time.Millisecond, 2500*time.Millisecond), servers...)
+		r.director.sleep(6 * time.Second)
 	}
 }
 
 func TestSilenceThatIsNoHangReroutesNoServer(t *testing.T) {
+	try := func(name string, sidecars int, play func(*pacedRun)) {
+		t.Run(name, func(t *testing.T) {
+			explore(t, costlySeeds(2, 200), excuseScene(sidecars, func(r *pacedRun) {
+				r.watchAllServers()
+				play(r)
+				r.director.sleep(2 * time.Second)
+			}).run)
+		})
+	}
 	for name, play := range map[string]func(*pacedRun){
 		"short stalls": (*pacedRun).stallsBriefly, "distance": (*pacedRun).isDistant, "unknown scripts": (*pacedRun).runsUnknownScripts,
-		"saturation": (*pacedRun).isSaturated, "a starved proxy": (*pacedRun).starves, "a proxy that is cut off": (*pacedRun).isCutOff,
+		"saturation": (*pacedRun).isSaturated, "a starved proxy": (*pacedRun).starves,
 	} {
-		for prefix, sidecars := range map[string]int{"": 5, "sole, ": 0} {
-			t.Run(prefix+name, func(t *testing.T) {
-				explore(t, costlySeeds(2, 200), excuseScene(sidecars, func(r *pacedRun) {
-					r.watchAllServers()
-					play(r)
-					r.director.sleep(2 * time.Second)
-				}).run)
-			})
-		}
+		try(name, 5, play)
+		try("sole, "+name, 0, play)
 	}
+	try("a proxy that is cut off", 3, (*pacedRun).isCutOff)
 }
 
 // watchAllServers ends the run if any server goes out.
@@ -107,6 +111,24 @@ func (r *pacedRun) watchAllServers() {
 			}
 		}
 	})
+}
+
+func TestStallsThatRepeatThemselvesAreOnlyReroutedTwice(t *testing.T) {
+	for _, sidecars := range []int{0, 3} {
+		explore(t, costlySeeds(2, 100), paceScene{sidecars: sidecars, play: func(r *pacedRun) {
+			for range 5 {
+				r.victim.Loop.Stall(700 * time.Millisecond)
+				r.director.sleep(r.between(6*time.Second, 7*time.Second))
+			}
+			r.expectFalls(2)
+		}}.run)
+	}
+}
+
+func TestLongerRequestTimeoutDelaysNoReroute(t *testing.T) {
+	for _, sidecars := range []int{0, 3} {
+		explore(t, costlySeeds(2, 100), paceScene{sidecars, func(p *config.Pool) { p.Timeouts.Request = 4 * config.Second }, (*pacedRun).hangs}.run)
+	}
 }
 
 func TestOnlyProbesTakeAServerOutWithoutRerouteAfter(t *testing.T) {

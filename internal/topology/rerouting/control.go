@@ -224,8 +224,9 @@ func (c *Control) Dial(ctx context.Context, server int, addresses []string) {
 
 // Ping sends a PING to the server in a slot, and does not wait for the reply. If that is late, calls fail at once until the server answers.
 // In a pool that waits, Dial takes much longer to give up a slot's server that is frozen, because its kernel accepts the connection.
-func (c *Control) Ping(ctx context.Context, server int) {
-	c.send(ctx, []remote.Call{{Server: server, Args: []string{"PING"}}})
+// The result reports whether the PING has ended.
+func (c *Control) Ping(ctx context.Context, server int) (hasEnded func() bool) {
+	return c.send(ctx, []remote.Call{{Server: server, Args: []string{"PING"}}})[0].hasEnded
 }
 
 // PinAt implements topology.Settings.PinAt.

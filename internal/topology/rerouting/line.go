@@ -58,9 +58,10 @@ func (l *line) sending() sentCall {
 	if l.pending++; l.since == 0 {
 		l.since = now
 	}
-	if l.lookout != nil {
-		l.lookout.Asked(l.Address(), now)
+	if l.lookout == nil {
+		return sentCall{}
 	}
+	l.lookout.Asked(l.Address(), now)
 	return sentCall{l.Address(), now}
 }
 

@@ -23,9 +23,9 @@ func TestLimitOfCallsFollowsTheStallsOfTheirServer(t *testing.T) {
 		for range 2 {
 			l.sending()
 			now += c.silence
-			l.ended(c.failure)
+			l.ended(sentCall{}, c.failure)
 			l.sending()
-			l.ended(nil)
+			l.ended(sentCall{}, nil)
 		}
 		if l.sending(); l.opt.Request != c.want {
 			t.Errorf("%s twice, and the limit is %v, want %v", name, l.opt.Request, c.want)

@@ -1,7 +1,9 @@
 package rerouting
 
 import (
+	"cmp"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -89,7 +91,7 @@ func (l *Lookout) Ended(address string, f *backend.Failure, asked, now time.Dura
 	}
 	if silence := now - s.since; s.since != 0 && silence >= troubleDelay {
 		if s.troubled = now; silence <= longestStall {
-			s.delays.Note(now, silence)
+			s.delays.Note(now, max(silence, min(2*silence, s.delays.Slack(now)/2))) // one of half the usual length keeps the slack, too
 		}
 	}
 	if s.heard = now; f == nil {
@@ -112,13 +114,6 @@ func (l *Lookout) Forgive(address string, now time.Duration) {
 		s.heard = now
 		s.endSilence(now)
 	}
-}
-
-// IsAsked reports whether a request to a server is pending.
-func (l *Lookout) IsAsked(address string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.servers[address] != nil && l.servers[address].pending > 0
 }
 
 // NoteStall takes the time by which this process has woken too late.
@@ -152,6 +147,7 @@ func (l *Lookout) Look(w pace.World, pool *config.Pool, slots int, in func(slot 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	base, now := RerouteAfter(pool), w.Clock()
+	var all []*answers // by slot; made when it is needed
 	for slot := 0; slot < slots && base > 0; slot++ {
 		watched := in(slot)
 		s := l.servers[watched.Address]
@@ -162,12 +158,13 @@ func (l *Lookout) Look(w pace.World, pool *config.Pool, slots int, in func(slot 
 		if found.IsExcused = now-found.Began < watched.Facts.Excuse(time.Duration(pool.Timeouts.Slow)); found.IsExcused {
 			s.excused, s.isOverdue = now, false
 		} else if !s.isOverdue {
-			others, isTroubled := l.besides(slot, slots, in, now)
-			limit := base + s.delays.Slack(now) + l.stalls.Slack(now) + handshakeTrips*min(s.trips[0], s.trips[1])
-			if isTroubled {
-				limit += troubleFactor * base
+			if all == nil {
+				all = l.bySlot(slots, in)
 			}
-			s.isOverdue = mostAnswer(others, max(max(found.Began, s.excused)+limit, s.since+LateTime))
+			others := slices.Concat(all[:slot], all[slot+1:])
+			if s.isOverdue = mostAnswer(others, max(max(found.Began, s.excused)+l.limit(base, s, others, now), s.since+LateTime)); s.isOverdue {
+				s.delays.Note(now, now-found.Began) // a server that goes out may never answer this request
+			}
 		}
 		found.IsOverdue = s.isOverdue
 		silences = append(silences, found)
@@ -175,32 +172,48 @@ func (l *Lookout) Look(w pace.World, pool *config.Pool, slots int, in func(slot 
 	return silences
 }
 
-// besides returns the other servers in use. isTroubled is set if one is out or late, or if this process has just stood still.
-func (l *Lookout) besides(slot, slots int, in func(slot int) Watched, now time.Duration) (others []*answers, isTroubled bool) {
-	isRecent := func(at time.Duration) bool { return at != 0 && now-at < troubleTime }
-	isTroubled = isRecent(l.stalled)
-	for k := range slots {
-		switch watched := in(k); {
-		case k == slot || watched.Address == "":
+// isOut stands for a server that is out in the result of bySlot.
+var isOut = new(answers)
+
+// bySlot returns what is known of the server in each slot: nil if there is none, or isOut.
+func (l *Lookout) bySlot(slots int, in func(slot int) Watched) []*answers {
+	all := make([]*answers, slots)
+	for slot := range all {
+		switch watched := in(slot); {
+		case watched.Address == "":
 		case watched.IsOut:
-			isTroubled = true
+			all[slot] = isOut
 		default:
-			s := l.servers[watched.Address]
-			others = append(others, s)
-			isTroubled = isTroubled || s != nil && (isRecent(s.troubled) || s.pending > 0 && now-s.since >= troubleDelay)
+			all[slot] = cmp.Or(l.servers[watched.Address], new(answers))
 		}
 	}
-	return others, isTroubled
+	return all
 }
 
-// mostAnswer reports whether most of some servers have answered a request from a time on. A proxy that is starved or cut off has no such
-// answers, and one that has them has read all that came before. An element is nil if its server has not been asked.
+// limit returns for how long a server may be silent. base is health.reroute_after, and others is from bySlot.
+func (l *Lookout) limit(base time.Duration, s *answers, others []*answers, now time.Duration) time.Duration {
+	isRecent := func(at time.Duration) bool { return at != 0 && now-at < troubleTime }
+	isTroubled := func(other *answers) bool {
+		return other == isOut || other != nil && (isRecent(other.troubled) || other.pending > 0 && now-other.since >= troubleDelay)
+	}
+	if isRecent(l.stalled) || slices.ContainsFunc(others, isTroubled) {
+		base += troubleFactor * base
+	}
+	return base + s.delays.Slack(now) + l.stalls.Slack(now) + handshakeTrips*min(s.trips[0], s.trips[1])
+}
+
+// mostAnswer reports whether most servers in use have answered a request from a time on. servers is from bySlot. A proxy that is starved or
+// cut off has no such answers, and one that has them has read all that came before.
 func mostAnswer(servers []*answers, from time.Duration) bool {
-	count := 0
+	lead := 0
 	for _, s := range servers {
-		if s != nil && s.asked >= from {
-			count++
+		switch {
+		case s == nil || s == isOut:
+		case s.asked >= from:
+			lead++
+		default:
+			lead--
 		}
 	}
-	return 2*count > len(servers)
+	return lead > 0
 }

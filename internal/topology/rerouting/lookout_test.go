@@ -48,7 +48,7 @@ func (w *watch) timeToFall() time.Duration {
 		for _, s := range w.servers {
 			if !slices.Contains(w.mute, s.Address) {
 				w.answerAfter(s.Address, 0)
-			} else if !w.IsAsked(s.Address) {
+			} else if w.now == began {
 				w.Asked(s.Address, w.now)
 			}
 		}

@@ -25,9 +25,9 @@ func (r *Sole) noteWaiting(slot int) {
 
 // watchSilences marks the servers as down that keep commands waiting for too long, until ctx ends.
 func (r *Sole) watchSilences(ctx context.Context) {
-	w := r.control.World
+	w, pings := r.control.World, map[int]func() bool{}
 	for w.Wait(ctx, pace.Never, r.waiting) {
-		for ctx.Err() == nil && RerouteAfter(r.host.Config()) > 0 && r.reviewSilences(ctx) {
+		for ctx.Err() == nil && RerouteAfter(r.host.Config()) > 0 && r.reviewSilences(ctx, pings) {
 			due := w.Clock() + max(pingInterval, time.Duration(len(r.Layout().Servers))*pingTimePerServer)
 			w.Wait(ctx, due, nil)
 			r.lookout.NoteStall(w.Clock(), w.Clock()-due)
@@ -35,8 +35,8 @@ func (r *Sole) watchSilences(ctx context.Context) {
 	}
 }
 
-// reviewSilences is one step of watchSilences. It reports whether commands wait.
-func (r *Sole) reviewSilences(ctx context.Context) (commandsWait bool) {
+// reviewSilences is one step of watchSilences. It reports whether commands wait. pings has the latest result of Control.Ping, by slot.
+func (r *Sole) reviewSilences(ctx context.Context, pings map[int]func() bool) (commandsWait bool) {
 	w, pool, servers := r.control.World, r.host.Config(), r.Layout().Servers
 	watched := make([]Watched, len(servers))
 	for slot, s := range servers {
@@ -52,8 +52,8 @@ func (r *Sole) reviewSilences(ctx context.Context) (commandsWait bool) {
 	}
 	for slot, s := range watched {
 		commandsWait = commandsWait || isAwaited(slot)
-		if (len(silences) > 0 || isAwaited(slot)) && s.Address != "" && !s.IsOut && !r.lookout.IsAsked(s.Address) {
-			r.control.Ping(ctx, slot)
+		if (len(silences) > 0 || isAwaited(slot)) && s.Address != "" && !s.IsOut && (pings[slot] == nil || pings[slot]()) {
+			pings[slot] = r.control.Ping(ctx, slot)
 		}
 	}
 	return commandsWait

@@ -30,6 +30,7 @@ pool:
     health.interval: [50ms, 10m]
     health.timeout: [10ms, 1m]
     health.fall: [1, 100]
+    health.reroute_after: [200ms, 1m, 0]
     health.rise: [1, 100]
     health.hold: [0s, 1h]
     health.hold_max: [health.hold, 24h]
