@@ -194,8 +194,11 @@ func (a address) server() string {
 	return a.String()
 }
 
-// rerouteWarnings warns about settings that prevent rerouting, and about max_down_percent in a pool that does not reroute.
+// rerouteWarnings warns about settings that prevent rerouting, and about those for it that have no effect.
 func (v *validator) rerouteWarnings(path string, p *Pool, t *Topology) {
+	if after := p.Health.RerouteAfter; after != 0 && after != DefaultPool().Health.RerouteAfter && (!p.Reroutes() || p.MaxWait() == 0) {
+		v.problem(path+".health.reroute_after", "has no effect without on_node_down: reroute, or with timeouts.reroute: 0s")
+	}
 	switch n := len(p.Nodes); {
 	case !p.Reroutes() && p.Health.MaxDownPercent != DefaultPool().Health.MaxDownPercent:
 		v.problem(path+".health.max_down_percent", "has no effect without on_node_down: reroute")

@@ -92,8 +92,8 @@ func (v *validator) health(path string, h *Health) {
 	inRange(v, path+".interval", h.Interval, 50*Millisecond, 10*Minute)
 	inRange(v, path+".timeout", h.Timeout, 10*Millisecond, Minute)
 	inRange(v, path+".fall", h.Fall, 1, 100)
-	if h.RerouteAfter != 0 {
-		inRange(v, path+".reroute_after", h.RerouteAfter, 200*Millisecond, Minute)
+	if after, least := h.RerouteAfter, 200*Millisecond; after != 0 && (after < least || after > Minute) {
+		v.problem(path+".reroute_after", "must be 0s, or %v to %v, is %v", least, Minute, after)
 	}
 	inRange(v, path+".rise", h.Rise, 1, 100)
 	inRange(v, path+".hold", h.Hold, 0, Hour)

@@ -46,8 +46,8 @@ type warming struct {
 	homeTime time.Time
 	timeRead time.Duration
 	copied   int
-	// isRefused is set once the account turns out to lack a command.
-	isRefused bool
+	// refusal ends the copy, unless it is nil.
+	refusal error
 }
 
 // warmUp copies keys to server i, which has its marker. served is the view in which they have been rerouted, and their record must be sealed
@@ -70,7 +70,9 @@ func (c *Controller) warmUp(i int, served router.View) (err error) {
 	err = c.together(holders, func(k int) error {
 		return c.together(c.refuges().List(), func(refuge int) error { return w.copyFrom(ctx, part{k, refuge}) })
 	})
-	if err == nil && w.copied > 0 {
+	if w.refusal != nil {
+		c.log(i).Warn("rerouted keys are not copied home: run ringmain check --servers", "cause", w.refusal)
+	} else if err == nil && w.copied > 0 {
 		c.log(i).Info("rerouted keys are copied home", "keys", w.copied)
 	}
 	return err
@@ -96,7 +98,7 @@ func (w *warming) copyFrom(ctx context.Context, from part) error {
 			return nil
 		}
 		writes := w.read(from, w.selectSmall(from, w.selectOwn(from, page.Keys)))
-		if ctx.Err() != nil || w.isRefused {
+		if ctx.Err() != nil || w.refusal != nil {
 			return nil
 		}
 		taken, err := w.restore(writes)
@@ -122,11 +124,17 @@ func (w *warming) ask(from part, keys []string, commands func(key string) [][]st
 		}
 	}
 	w.reader.callAll(calls)
-	w.isRefused = w.isRefused || slices.ContainsFunc(calls, func(k remote.Call) bool {
-		_, err := k.Result()
-		return remote.IsRefusal(err)
-	})
+	w.noteRefusal(calls)
 	return calls
+}
+
+// noteRefusal sets refusal if the account lacks the command of a call.
+func (w *warming) noteRefusal(calls []remote.Call) {
+	for _, k := range calls {
+		if _, err := k.Result(); remote.IsRefusal(err) {
+			w.refusal = err
+		}
+	}
 }
 
 // selectSmall returns the keys of up to maxWarmSize.
@@ -164,6 +172,7 @@ func (w *warming) read(from part, keys []string) (writes []remote.Call) {
 // restore sends the results of read, and returns how many keys the home has taken. It returns an error unless each has had an answer.
 func (w *warming) restore(writes []remote.Call) (taken int, err error) {
 	w.c.callAll(writes)
+	w.noteRefusal(writes)
 	for _, k := range writes {
 		switch _, failure := k.Result(); {
 		case k.Err != nil:
