@@ -111,7 +111,7 @@ func TestDatabasesStayApartWhileTheirKeysAreRerouted(t *testing.T) {
 
 		c.setOut("undrain")
 		answersWith(t, zero, "MGET "+key+"a "+key+"b", "new0\r\n$4\r\nold0")
-		answersWith(t, one, "MGET "+key+"a "+key+"b "+key+"s", "old1\r\n$4\r\nnew1\r\n$4\r\nnew1")
+		answersWith(t, one, "MGET "+key+"a "+key+"b "+key+"s", "old1\r\n$5\r\nnewer\r\n$4\r\nnew1")
 
 		c.setOut("drain")
 		answersWith(t, one, "DBSIZE", ":0\r\n")

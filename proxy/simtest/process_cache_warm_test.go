@@ -66,20 +66,30 @@ func outlivesItsTTL(s *cacheScene) {
 	s.takeAway(nodeA)
 	s.require("the key is written", s.try(s.main, func() []string { return append(s.setKey(), "PX", "5000") }))
 	expired := s.w.Now() + 5*time.Second
-	s.returnUntil(func(q query) bool { return q.is("PTTL") })
-	s.servers[nodeB].Loop.Stall(50 * time.Millisecond)
+	s.returnUntil(func(q query) bool { return q.is("MEMORY") })
+	s.delayWithin(60*time.Millisecond, func(q query) bool { return q.is("DUMP") })()
 	s.bringBack(nodeA)
 	s.require("the key is home", s.servers[nodeA].Has(0, s.key))
 	s.run(expired + 2*time.Millisecond - s.w.Now())
 	s.require("the key has expired", !s.servers[nodeA].Has(0, s.key))
 }
 
-// restoreIsLate keeps a RESTORE in the network until a client has written the key again.
+// restoreIsLate keeps a RESTORE in the network until a client has written the key again. For a while, the coordinator cannot close
+// that connection.
 func restoreIsLate(s *cacheScene) {
 	s.writeInOutage()
 	s.returnUntil(query.beginsCopy)
 	release := s.delayNext(query.restores)
-	s.bringBack(nodeA)
+	reconnect := s.addRule(func(q query) []byte {
+		if q.to == nodeA && q.isFrom(s.main) && q.isFromRerouter() && !q.restores() {
+			return q.reset()
+		}
+		return nil
+	})
+	if !s.w.RunUntil(func() bool { return s.follower.statuses[nodeA].InUse }, 3*time.Second) {
+		reconnect()
+		s.bringBack(nodeA)
+	}
 	s.write(s.follower)
 	release()
 	s.read(s.follower)

@@ -241,9 +241,14 @@ type commandDelay struct {
 
 // delayNext keeps certain commands of the next 200 ms in the network, until release is called.
 func (s *cacheScene) delayNext(hits func(query) bool) (release func()) {
+	return s.delayWithin(200*time.Millisecond, hits)
+}
+
+// delayWithin is delayNext for another time.
+func (s *cacheScene) delayWithin(span time.Duration, hits func(query) bool) (release func()) {
 	d := &commandDelay{hits: hits}
 	s.delayed = d
-	s.run(200 * time.Millisecond)
+	s.run(span)
 	s.require("a command is on its way", len(d.conns) > 0)
 	s.delayed = nil
 	return func() {
