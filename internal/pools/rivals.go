@@ -16,13 +16,15 @@ const claimTime = 3 * time.Second
 func (h host) ClaimServers(ctx context.Context, list []state.Listed, rivals *peers.Rivals) (_ peers.Verdict, release func()) {
 	nodes, addresses := serversIn(list)
 	world, lookouts, claim := h.all.world, h.access.Load().Lookouts(addresses), peers.Name(peers.ControlName(0))
+	// All claims have one name, and that of a dead machine stays open. This member's has just asked for the list.
+	isOwn := func(conn peers.Conn) bool { return conn.Name == claim && conn.Idle == 0 }
 	judge := func(isClaimed bool) peers.Verdict {
 		look := peers.Look{Began: world.Clock()}
 		var lists [][]peers.Conn
 		lists, look.Partial = lookouts.List(ctx)
 		look.Ended = world.Clock()
 		for i, conns := range lists {
-			if own := slices.IndexFunc(conns, func(conn peers.Conn) bool { return conn.Name == claim }); isClaimed && own >= 0 {
+			if own := slices.IndexFunc(conns, isOwn); isClaimed && own >= 0 {
 				conns = slices.Delete(conns, own, own+1)
 			}
 			manages := peers.Managers(conns, h.all.incarnation)

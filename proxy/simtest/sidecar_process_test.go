@@ -113,15 +113,19 @@ func (p *sidecar) leave() {
 		p.endApplications()
 		p.pace.Go(p.stop)
 	case way == 2:
-		p.r.note("%s vanishes with its machine, and leaves its connections open", p.host)
-		for _, host := range p.r.servers {
-			p.r.w.Partition(p.host, host.Loop.Host(), true)
-		}
-		p.kill()
+		p.vanish()
 	default:
 		p.r.note("%s is killed", p.host)
 		p.kill()
 	}
+}
+
+func (p *sidecar) vanish() {
+	p.r.note("%s vanishes with its machine, and leaves its connections open", p.host)
+	for _, host := range p.r.servers {
+		p.r.w.Partition(p.host, host.Loop.Host(), true)
+	}
+	p.kill()
 }
 
 // stop makes the calls of App.drain and App.stop.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"ringmain/internal/peers"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -40,6 +41,28 @@ func TestSidecarsKeepTheirPromisesWhileTheyAndTheirServersAreReplaced(t *testing
 	if n := runs.Load(); n > 10 && searches.Load() < n { // only half of the runs have any
 		t.Error("the applications complete too few searches to prove anything")
 	}
+}
+
+func TestSidecarsBeginAfterTheFirstHasVanishedWithItsClaim(t *testing.T) {
+	explore(t, tier.Seeds(3, 100), func(seed uint64, trace io.Writer) error {
+		return errorOf(runSidecars(seed, trace, nil, func(r *sidecarRun) {
+			host, claimed := r.cache[0], false
+			watch := host.OnExecute
+			host.OnExecute = func(id int64, args [][]byte) {
+				watch(id, args)
+				claimed = claimed || string(args[len(args)-1]) == peers.Name(peers.ControlName(0))
+			}
+			first := r.addSidecar()
+			r.await(func() string {
+				if !claimed {
+					return "no sidecar claims the servers"
+				}
+				return ""
+			})
+			first.vanish()
+			r.startFleet(1 + r.w.Rand().IntN(4))
+		}))
+	})
 }
 
 func TestRunsOfSidecarsDependOnlyOnTheSeed(t *testing.T) {
